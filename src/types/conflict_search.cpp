@@ -51,7 +51,7 @@ class ConflictSearch {
                  std::string_view id, const DocRow& row, const PendingSearch& changes)
       : state_(state), source_(source), context_(context), id_(id), row_(row), changes_(changes) {}
 
-  Result<DocConflicts> run(DocConflicts known) {
+  Result<FoundConflicts> run(DocConflicts known) {
     PTWOP_TRY(const Rank from, first_to_replay());
     const bool is_past_undone = std::ranges::any_of(
         changes_.undone, [this](const OpId& op) { return is_past(op.time >> 16); });
@@ -78,15 +78,15 @@ class ConflictSearch {
       // With the `put` that follows it, an `over` is one write.
       if (word == DocWord::over && i + 1 < ops.size() && ops[i + 1].second == DocWord::put &&
           in_one_node(rank, ops[i + 1].first)) {
-        std::erase_if(open_, [&over = ops[i].first](const auto& one) {
-          return one.second.is_deletion() && one.second.rank < over;
-        });
+        const Rank& over = ops[i].first;
+        end_each(over, [&](const Value& one) { return one.is_deletion() && one.rank < over; });
         continue;
       }
       PTWOP_TRY(const auto edit, read(rank));
       PTWOP_CHECK(replay(*edit));
     }
-    return conclude(std::move(known));
+    PTWOP_TRY(DocConflicts open, conclude(std::move(known)));
+    return FoundConflicts{std::move(open), std::move(ended_)};
   }
 
  private:
@@ -238,6 +238,15 @@ class ConflictSearch {
     return true;
   }
 
+  Open::iterator end_value(const Rank& by, Open::iterator at) {
+    if (at->second.is_lost && at->second.learned_ms) ended_[by.id].push_back(std::move(at->second));
+    return open_.erase(at);
+  }
+  void end_each(const Rank& by, const auto& is_ended) {
+    for (auto at = open_.begin(); at != open_.end();)
+      at = is_ended(at->second) ? end_value(by, at) : std::next(at);
+  }
+
   /// Lets `edit` meet the values at, above and below `path`.
   Result<void> overwrite(Edit& edit, bool is_void, const Path& path) {
     for (const BytesView above : path_prefixes(path))
@@ -245,7 +254,7 @@ class ConflictSearch {
            at != open_.end() &&
            (above == path ? at->first.starts_with(path) : at->first == above);) {
         PTWOP_TRY(const bool stays, survives(edit, is_void, at->second));
-        at = stays ? std::next(at) : open_.erase(at);
+        at = stays ? std::next(at) : end_value(edit.rank, at);
       }
     return {};
   }
@@ -273,9 +282,8 @@ class ConflictSearch {
     if (edit.word != DocWord::patch || fields.size() != 1) return false;
     const auto& [path, value] = *fields.begin();
     if (!value.empty() || path.size() < 2 || !path.substr(2).starts_with(kKeepPrefix)) return false;
-    std::erase_if(open_, [marker = path.substr(2)](const auto& one) {
-      return one.second.marker() == marker;
-    });
+    end_each(edit.rank,
+             [marker = path.substr(2)](const Value& one) { return one.marker() == marker; });
     return true;
   }
 
@@ -336,6 +344,7 @@ class ConflictSearch {
   const PendingSearch& changes_;
   const Path marker_ = member_path({}, kAddsMember);
   Open open_;
+  std::map<OpId, std::vector<DocConflict>> ended_;
   uint64_t over_ = 0;         ///< The stamp of the last operation that ended the document...
   bool is_released_ = false;  ///< ...and whether that was the release of its last holder.
 };
@@ -358,11 +367,11 @@ bool can_be_lost(const ConflictContext& context, BytesView path) {
   return path[2] != kWeakPrefix.front() && path != member_path({}, kAddsMember);
 }
 
-Result<DocConflicts> search_conflicts(const StateReader& state, const NodeSource& source,
-                                      const ConflictContext& context, std::string_view id,
-                                      const PendingSearch& changes, DocConflicts known) {
+Result<FoundConflicts> search_conflicts(const StateReader& state, const NodeSource& source,
+                                        const ConflictContext& context, std::string_view id,
+                                        const PendingSearch& changes, DocConflicts known) {
   PTWOP_TRY(const auto row, Document::row(state, id));
-  if (!row) return known;
+  if (!row) return FoundConflicts{std::move(known), {}};
   return ConflictSearch(state, source, context, id, *row, changes).run(std::move(known));
 }
 

@@ -1,5 +1,6 @@
 // Finds a document's conflicts by replaying its operations in rank order (types/README.md).
 #pragma once
+#include <map>
 #include <set>
 
 #include "types/doc_conflicts.h"
@@ -33,9 +34,14 @@ struct PendingSearch {
   std::set<OpId> applied = {}, undone = {};  ///< May be incomplete if no conflict is known.
 };
 
+struct FoundConflicts {
+  DocConflicts open;
+  std::map<OpId, std::vector<DocConflict>> ended;  ///< Known ones, by the write that ended them.
+};
+
 /// Returns the conflicts of a document that had the `known` ones before the `changes`.
-Result<DocConflicts> search_conflicts(const StateReader& state, const NodeSource& source,
-                                      const ConflictContext& context, std::string_view id,
-                                      const PendingSearch& changes, DocConflicts known);
+Result<FoundConflicts> search_conflicts(const StateReader& state, const NodeSource& source,
+                                        const ConflictContext& context, std::string_view id,
+                                        const PendingSearch& changes, DocConflicts known);
 
 }  // namespace ptwop::types

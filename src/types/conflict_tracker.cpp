@@ -25,37 +25,50 @@ void ConflictTracker::note_concurrent(std::string_view id, const Rank& rank) {
 
 void ConflictTracker::note_undone(std::string_view id, const OpId& op) {
   note_concurrent(id, {});
-  if (count_ > 0 && !PTWOP_MUTANT(revoked_conflict_stays)) due_.find(id)->second.undone.insert(op);
+  if (!is_empty() && !PTWOP_MUTANT(revoked_conflict_stays)) due_.find(id)->second.undone.insert(op);
 }
 
 Result<void> ConflictTracker::update(State& state, const NodeSource& source,
                                      const ConflictContext& context) {
+  const ConflictCutoffs cutoffs{PTWOP_MUTANT(purged_conflict_stays) ? 0 : context.purged_ms};
   for (const auto& [id, due] : std::exchange(due_, {})) {
     PTWOP_TRY(const auto stored, state.get(Space::index, conflicts_key(id)));
     PTWOP_TRY(const DocConflicts before, decode_conflicts(stored.value_or(Bytes())));
     DocConflicts known = before;
-    std::erase_if(known.lost, [&undone = due.undone](const DocConflict& one) {
-      return undone.contains(one.rank.id);
-    });
-    PTWOP_TRY(known, search_conflicts(state, source, context, id, due, std::move(known)));
-    PTWOP_CHECK(store(state, id, before, std::move(known), context.purged_ms));
+    if (!due.undone.empty()) PTWOP_CHECK(undo_conflicts(state, id, due.undone, known));
+    PTWOP_TRY(FoundConflicts found, search_conflicts(state, source, context, id, due, known));
+    for (auto& [by, lost] : found.ended) {
+      DocConflicts ended{std::move(lost), known.deleted, known.deleted_ms};
+      PTWOP_CHECK(add_ended_conflicts(state, id, by, std::move(ended), cutoffs));
+      has_ended_ = true;
+    }
+    cutoffs.apply_to(found.open);
+    PTWOP_CHECK(store(state, id, before, found.open));
   }
   return {};
 }
 
-Result<void> ConflictTracker::expire(State& state, std::optional<std::string>& cursor,
-                                     uint64_t cutoff_ms, const ConflictContext& context) {
-  PTWOP_TRY(const ConflictPage page,
-            conflicted_docs(state, {}, std::exchange(cursor, {}), limits::kPageMax));
-  for (const auto& [id, before] : page) {
-    PTWOP_TRY(const bool is_hidden, has_expired(state, id, context.now_ms));
-    DocConflicts after = before;
-    std::erase_if(after.lost,
-                  [&](const DocConflict& one) { return is_hidden || one.learned_ms < cutoff_ms; });
-    PTWOP_CHECK(store(state, id, before, std::move(after), context.purged_ms));
-    cursor = id;
+Result<bool> ConflictTracker::expire(State& state, std::optional<Bytes>& cursor,
+                                     ConflictCutoffs cutoffs, uint64_t now_ms) {
+  if (PTWOP_MUTANT(purged_conflict_stays)) cutoffs.purged_ms = 0;
+  if (!cursor || cursor->starts_with(kConflictPrefix)) {
+    const BytesView last = cursor ? BytesView(*cursor).substr(kConflictPrefix.size()) : "";
+    PTWOP_TRY(const ConflictPage page,
+              conflicted_docs(state, {}, std::string(last), limits::kPageMax));
+    const uint64_t count_before = count_;
+    for (const auto& [id, before] : page) {
+      PTWOP_TRY(const bool is_hidden, has_expired(state, id, now_ms));
+      DocConflicts after = is_hidden ? DocConflicts() : before;
+      cutoffs.apply_to(after);
+      PTWOP_CHECK(store(state, id, before, after));
+      cursor = conflicts_key(id);
+    }
+    if (!page.empty()) return count_ < count_before;
+    cursor.reset();
   }
-  return {};
+  PTWOP_TRY(const bool has_erased, expire_ended_conflicts(state, cursor, cutoffs));
+  PTWOP_TRY(has_ended_, has_ended_conflicts(state));
+  return has_erased;
 }
 
 Result<void> ConflictTracker::erase(State& state, std::string_view id,
@@ -63,14 +76,11 @@ Result<void> ConflictTracker::erase(State& state, std::string_view id,
   PTWOP_TRY(const DocConflicts before, doc_conflicts(state, id));
   DocConflicts after = before;
   std::erase(after.lost, conflict);
-  return store(state, id, before, std::move(after), 0);
+  return store(state, id, before, after);
 }
 
 Result<void> ConflictTracker::store(State& state, std::string_view id, const DocConflicts& before,
-                                    DocConflicts after, uint64_t purged_ms) {
-  if (PTWOP_MUTANT(purged_conflict_stays)) purged_ms = 0;
-  std::erase_if(after.lost, [&](const DocConflict& one) { return one.lost_ms < purged_ms; });
-  if (after.deleted_ms < purged_ms) after.deleted.clear();
+                                    const DocConflicts& after) {
   const auto write = [&state](BytesView key, Bytes row) {
     return row.empty() ? state.erase(Space::index, key)
                        : state.put(Space::index, key, std::move(row));

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "types/conflict_search.h"
+#include "types/ended_conflicts.h"
 
 namespace ptwop::types {
 
@@ -11,9 +12,12 @@ class ConflictTracker {
  public:
   Result<void> load(const StateReader& state) {
     PTWOP_TRY(count_, count_conflicts(state));
+    PTWOP_TRY(has_ended_, has_ended_conflicts(state));
     return {};
   }
   uint64_t count() const { return count_; }
+  /// True if no conflict is stored, neither open nor ended.
+  bool is_empty() const { return count_ == 0 && !has_ended_; }
 
   /// Call when the operation at `rank` is applied. It may end a conflict.
   Result<void> note_applied(const StateReader& state, std::string_view id, const Rank& rank);
@@ -25,18 +29,20 @@ class ConflictTracker {
   /// Call before the commit, and before compaction. No document may await its rebuild.
   Result<void> update(State& state, const NodeSource& source, const ConflictContext& context);
 
-  /// Erases the conflicts that a purge covers, that were learned before `cutoff_ms`, or whose
-  /// document has expired. Takes one page after `cursor`, which is unset again at the end.
-  Result<void> expire(State& state, std::optional<std::string>& cursor, uint64_t cutoff_ms,
-                      const ConflictContext& context);
+  /// Erases the conflicts that the `cutoffs` cover, and the open ones whose document has expired.
+  /// Takes one page at the key `cursor`, which is unset again at the end. Returns true if it has
+  /// erased something.
+  Result<bool> expire(State& state, std::optional<Bytes>& cursor, ConflictCutoffs cutoffs,
+                      uint64_t now_ms);
   Result<void> erase(State& state, std::string_view id, const DocConflict& conflict);
 
  private:
   Result<void> store(State& state, std::string_view id, const DocConflicts& before,
-                     DocConflicts after, uint64_t purged_ms);
+                     const DocConflicts& after);
 
   std::map<std::string, PendingSearch, std::less<>> due_;
   uint64_t count_ = 0;
+  bool has_ended_ = false;  ///< May stay true until `expire` reaches its end.
 };
 
 }  // namespace ptwop::types

@@ -18,7 +18,7 @@
 //   p path → the winning patch of the path, unless a later patch overwrote an ancestor
 //   m → empty: the document must be rebuilt, after an undo or a late arrival
 // The index also has `h` holder id → empty for each holder, the expiry queue (keys.h), the
-// secondary indexes (doc_index.h) and the conflicts (doc_conflicts.h).
+// secondary indexes (doc_index.h) and the conflicts (doc_conflicts.h, ended_conflicts.h).
 #pragma once
 #include <functional>
 #include <map>

@@ -9,7 +9,7 @@
 #include "ipld/dag_cbor.h"
 #include "memory_state.h"
 #include "types/count.h"
-#include "types/doc_conflicts.h"
+#include "types/ended_conflicts.h"
 #include "types/kv.h"
 #include "types/log.h"
 #include "types/lww.h"
@@ -458,7 +458,8 @@ std::string Model::compare_replayed(const types::StateReader& state) const {
     std::optional<Bytes> differing;
     const auto read = state.scan(space, {}, {}, false, [&](BytesView key, BytesView value) {
       // Conflicts hold the time of their arrival. tables_sim compares them with its model.
-      if (type_ == "doc" && space == types::Space::index && key.starts_with(types::kConflictPrefix))
+      if (type_ == "doc" && space == types::Space::index &&
+          (key.starts_with(types::kConflictPrefix) || key.starts_with(types::kEndedConflictPrefix)))
         return true;
       if (row == rows.end() || row->first != key || row->second != value)
         differing = row == rows.end() ? key : std::min<BytesView>(key, row->first);

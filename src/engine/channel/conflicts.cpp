@@ -26,7 +26,7 @@ Result<void> Conflicts::load() {
 }
 
 uint64_t Conflicts::due_ms() const {
-  if (count() == 0) return UINT64_MAX;
+  if (tracker_.is_empty()) return UINT64_MAX;
   const bool has_purge = last_purge_ms(*membership_, world_.trusted_ms()) > purged_ms_;
   return cursor_ || has_purge ? 0 : next_sweep_ms_;
 }
@@ -37,7 +37,7 @@ Result<void> Conflicts::advance() {
     ChannelState state = applier_.state();
     PTWOP_CHECK(tracker_.update(state, *applier_.make_source(nullptr), context()));
   }
-  if (count() == 0) cursor_.reset();
+  if (tracker_.is_empty()) cursor_.reset();
   return due_ms() <= world_.now_ms() ? sweep() : Result<void>();
 }
 
@@ -47,15 +47,18 @@ Result<void> Conflicts::sweep() {
   const types::ConflictContext now = context();
   if (std::exchange(purged_ms_, now.purged_ms) < now.purged_ms) cursor_.reset();
   ChannelState state = applier_.state();
-  const uint64_t before = count();
   const bool keeps_no_history = membership_->kept().history_ms == 0;
-  const uint64_t cutoff_ms = keeps_no_history ? due_boundary_ms(*membership_, now.now_ms) : 0;
-  PTWOP_CHECK(tracker_.expire(state, cursor_, cutoff_ms, now));
-  has_erased_ |= count() < before;
-  if (cursor_ && count() > 0) return {};
+  const uint64_t cutoff_ms = due_boundary_ms(*membership_, now.now_ms);
+  const types::ConflictCutoffs cutoffs{.purged_ms = now.purged_ms,
+                                       .learned_ms = keeps_no_history ? cutoff_ms : 0,
+                                       .ended_ms = cutoff_ms};
+  PTWOP_TRY(const bool has_erased, tracker_.expire(state, cursor_, cutoffs, now.now_ms));
+  has_erased_ |= has_erased;
+  if (cursor_ && !tracker_.is_empty()) return {};
   next_sweep_ms_ = world_.now_ms() + kConflictSweepMs;
   if (std::exchange(has_erased_, false))
-    world_.reclaim(Table::index, channel_prefix(core_.number).append(types::kConflictPrefix));
+    for (const BytesView rows : {types::kConflictPrefix, types::kEndedConflictPrefix})
+      world_.reclaim(Table::index, channel_prefix(core_.number).append(rows));
   return {};
 }
 

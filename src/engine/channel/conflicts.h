@@ -22,7 +22,7 @@ class Conflicts : ChannelReader {
   uint64_t due_ms() const;  ///< Monotonic time.
   /// True if no conflict is left that the purge at `before_ms` covers.
   bool is_purged(uint64_t before_ms) const {
-    return count() == 0 || (purged_ms_ >= before_ms && !cursor_);
+    return tracker_.is_empty() || (purged_ms_ >= before_ms && !cursor_);
   }
 
  private:
@@ -30,7 +30,7 @@ class Conflicts : ChannelReader {
 
   Applier& applier_;
   types::ConflictTracker tracker_;
-  std::optional<std::string> cursor_;  ///< Set during a sweep.
+  std::optional<Bytes> cursor_;        ///< Set during a sweep.
   uint64_t purged_ms_ = 0;             ///< The last purge when the last sweep began.
   uint64_t next_sweep_ms_ = 0;
   bool has_erased_ = false;  ///< In this sweep.

@@ -20,9 +20,9 @@ struct Devices {
     put(1, R"({"status":"open","lines":{"a":{"n":1}}})");
     meet();
   }
-  Placed write(int device, Bytes op) { return write(device, std::vector{std::move(op)}); }
-  /// Writes one node, and returns its last operation.
-  Placed write(int device, std::vector<Bytes> ops) {
+  Placed write(int device, Bytes op) { return write(device, std::vector{std::move(op)}).back(); }
+  /// Writes one node.
+  std::vector<Placed> write(int device, std::vector<Bytes> ops) {
     list::ClockMap& seen = seen_by[device];
     auto placed =
         channel.node(device, ++all[list_id(device)].number, time += 1 << 16, std::move(ops), seen);
@@ -34,13 +34,16 @@ struct Devices {
       channel.apply(one);
     }
     update();
-    return placed.back();
+    return placed;
   }
   void update() { REQUIRE(tracker.update(channel.state, channel.source, context)); }
-  void revoke(Placed placed) {
+  void revoke(const Placed& placed) { revoke(std::vector{placed}); }
+  void revoke(const std::vector<Placed>& node) {
     const types::Causality causality{{}, tracker};
-    placed.at.causality = &causality;
-    channel.undo(placed);
+    for (Placed placed : node) {
+      placed.at.causality = &causality;
+      channel.undo(placed);
+    }
     update();
   }
   /// Erases an operation as compaction does, and moves the window's start past all writes so far.
@@ -51,9 +54,10 @@ struct Devices {
     context.since_ms = (time >> 16) + 1;
     context.saw_compaction = [](const auto&, const auto&) { return true; };
   }
-  void expire(uint64_t cutoff_ms) {
-    std::optional<std::string> cursor;
-    do REQUIRE(tracker.expire(channel.state, cursor, cutoff_ms, context));
+  void expire(uint64_t learned_ms, uint64_t ended_ms = 0) {
+    const types::ConflictCutoffs cutoffs{context.purged_ms, learned_ms, ended_ms};
+    std::optional<Bytes> cursor;
+    do REQUIRE(tracker.expire(channel.state, cursor, cutoffs, context.now_ms));
     while (cursor);
   }
   void resolve(bool restore) {
@@ -263,6 +267,56 @@ TEST_CASE_FIXTURE(Devices, "conflicts: one outlasts its operation") {
     seen_by[2] = {{list_id(3), all[list_id(3)]}};
     patch(2, R"({"status":"late"})");
   }
+  CHECK(conflicts() == "");
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: one returns if the write that ended it is undone") {
+  const Placed loser = patch(1, R"({"status":"paid"})");
+  SUBCASE("in a document") { patch(2, R"({"status":"late"})"); }
+  SUBCASE("in a deleted document") { write(2, types::doc_del_op("d")); }
+  meet();
+  compact(loser);
+  const types::DocConflicts listed = stored();
+  REQUIRE(conflicts() == R"(/status="paid"@1)");
+  const Bytes keeping = types::keeping_patch(listed.lost[0].marker());
+  for (const Bytes& op : {types::doc_patch_op("d", cbor(R"({"status":"sent"})")),
+                          types::doc_patch_op("d", keeping), types::doc_del_op("d")}) {
+    const std::vector<Placed> ending = write(3, *types::doc_ops_upon(channel.state, {op}, 0));
+    REQUIRE(conflicts() == "");
+    revoke(ending);
+    CHECK(types::encode(stored()) == types::encode(listed));
+  }
+}
+
+TEST_CASE_FIXTURE(Devices, "conflicts: what keeps an ended one from returning") {
+  const Placed loser = patch(1, R"({"status":"paid"})");
+  patch(2, R"({"status":"late"})");
+  meet();
+  const Placed ending = patch(3, R"({"status":"sent"})");
+  const auto has_lost_value = [this] {
+    return std::ranges::any_of(channel.state.index, [](const auto& row) {
+      return row.second.find("paid") != Bytes::npos;
+    });
+  };
+  SUBCASE("the revocation of the lost write") { revoke(loser); }
+  SUBCASE("with the lost write compacted") {
+    compact(loser);
+    const uint64_t ended_ms = ending.at.id.time >> 16;
+    expire(1'000, ended_ms);
+    REQUIRE(has_lost_value());
+    SUBCASE("another write that ends it") { patch(2, R"({"status":"gone"})"); }
+    SUBCASE("its erasure") {
+      SUBCASE("by a purge") {
+        context.purged_ms = ended_ms;
+        expire(0);
+      }
+      SUBCASE("by a cutoff after its arrival") { expire(1'001); }
+      SUBCASE("by a cutoff after its end") { expire(0, ended_ms + 1); }
+      CHECK_FALSE(has_lost_value());
+      CHECK(tracker.is_empty());
+    }
+  }
+  revoke(ending);
   CHECK(conflicts() == "");
 }
 
