@@ -114,7 +114,8 @@ class OwnTablesWorld {
       for (ModelRow& row : rows_in(result))
         if (from > 0) filled_.insert(row["born"]);
     for (auto& [write, devices] : unread_)
-      if (write.second <= version && !hidden.contains(write.first)) devices.erase(i);
+      if (from < write.second && write.second <= version && !hidden.contains(write.first))
+        devices.erase(i);
     for (size_t step = version + 1; from == 0 && step < kVersions.size(); ++step)
       unread_[{"0", step}].insert(i);  // The seed.
   }
