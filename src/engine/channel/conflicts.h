@@ -30,8 +30,8 @@ class Conflicts : ChannelReader {
 
   Applier& applier_;
   types::ConflictTracker tracker_;
-  std::optional<Bytes> cursor_;        ///< Set during a sweep.
-  uint64_t purged_ms_ = 0;             ///< The last purge when the last sweep began.
+  std::optional<Bytes> cursor_;  ///< Set during a sweep.
+  uint64_t purged_ms_ = 0;       ///< The last purge when the last sweep began.
   uint64_t next_sweep_ms_ = 0;
   bool has_erased_ = false;  ///< In this sweep.
 };
