@@ -81,16 +81,12 @@ Result<void> ConflictTracker::erase(State& state, std::string_view id,
 
 Result<void> ConflictTracker::store(State& state, std::string_view id, const DocConflicts& before,
                                     const DocConflicts& after) {
-  const auto write = [&state](BytesView key, Bytes row) {
-    return row.empty() ? state.erase(Space::index, key)
-                       : state.put(Space::index, key, std::move(row));
-  };
   Bytes row = encode(after);
   if (row == encode(before)) return {};
   // Only damage can make the count too small.
   count_ += after.lost.size() - std::min<uint64_t>(count_, before.lost.size());
-  PTWOP_CHECK(write(conflicts_key(id), std::move(row)));
-  return write(kConflictPrefix, count_ ? be64(count_) : Bytes());
+  PTWOP_CHECK(write_conflict_row(state, conflicts_key(id), std::move(row)));
+  return write_conflict_row(state, kConflictPrefix, count_ ? be64(count_) : Bytes());
 }
 
 }  // namespace ptwop::types

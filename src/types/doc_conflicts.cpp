@@ -61,6 +61,11 @@ Result<DocConflicts> decode_conflicts(BytesView stored) {
   return out;
 }
 
+Result<void> write_conflict_row(State& state, BytesView key, Bytes value) {
+  return value.empty() ? state.erase(Space::index, key)
+                       : state.put(Space::index, key, std::move(value));
+}
+
 Result<uint64_t> count_conflicts(const StateReader& state) {
   PTWOP_TRY(const auto stored, state.get(Space::index, kConflictPrefix));
   if (stored && stored->size() != sizeof(uint64_t)) return corrupt_state("doc");

@@ -50,6 +50,8 @@ inline Bytes conflicts_key(std::string_view id) { return Bytes(kConflictPrefix).
 /// Both use an empty string for a document without conflicts.
 Bytes encode(const DocConflicts& conflicts);
 Result<DocConflicts> decode_conflicts(BytesView stored);
+/// Erases the row if `value` is empty.
+Result<void> write_conflict_row(State& state, BytesView key, Bytes value);
 
 Result<uint64_t> count_conflicts(const StateReader& state);
 Result<DocConflicts> doc_conflicts(const StateReader& state, std::string_view id);

@@ -31,8 +31,7 @@ Result<bool> save_ended_row(State& state, EndedRow row, const ConflictCutoffs& c
   cutoffs.apply_to(row.conflicts);
   Bytes value = encode(row.conflicts);
   if (value == row.stored) return false;
-  PTWOP_CHECK(value.empty() ? state.erase(Space::index, row.key)
-                            : state.put(Space::index, row.key, std::move(value)));
+  PTWOP_CHECK(write_conflict_row(state, row.key, std::move(value)));
   return true;
 }
 

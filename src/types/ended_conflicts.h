@@ -11,6 +11,11 @@ namespace ptwop::types {
 
 inline constexpr BytesView kEndedConflictPrefix = "e";
 
+/// True for the keys of Space::index that belong to open or ended conflicts.
+inline bool is_conflict_key(BytesView key) {
+  return key.starts_with(kConflictPrefix) || key.starts_with(kEndedConflictPrefix);
+}
+
 /// Says which conflicts, open or ended, must be erased.
 struct ConflictCutoffs {
   uint64_t purged_ms = 0;   ///< Those that a purge at this time covers.

@@ -2476,10 +2476,8 @@ void Checker::check_all(const std::vector<size_t>& connected) {
       // Conflicts hold the time of their arrival. tables_sim compares them with its model.
       if (channels_.at(mirror.channel).type == "doc")
         std::erase_if(dump, [](const auto& row) {
-          const BytesView key = BytesView(row.first).substr(1);
           return row.first.starts_with(static_cast<char>(engine::Table::index)) &&
-                 (key.starts_with(types::kConflictPrefix) ||
-                  key.starts_with(types::kEndedConflictPrefix));
+                 types::is_conflict_key(BytesView(row.first).substr(1));
         });
       std::set<Bytes> alike = unshared_keys(mirror);
       for (const auto& [id, record] : mirror.lists)  // what went from one of them is in no index

@@ -458,8 +458,7 @@ std::string Model::compare_replayed(const types::StateReader& state) const {
     std::optional<Bytes> differing;
     const auto read = state.scan(space, {}, {}, false, [&](BytesView key, BytesView value) {
       // Conflicts hold the time of their arrival. tables_sim compares them with its model.
-      if (type_ == "doc" && space == types::Space::index &&
-          (key.starts_with(types::kConflictPrefix) || key.starts_with(types::kEndedConflictPrefix)))
+      if (type_ == "doc" && space == types::Space::index && types::is_conflict_key(key))
         return true;
       if (row == rows.end() || row->first != key || row->second != value)
         differing = row == rows.end() ? key : std::min<BytesView>(key, row->first);
