@@ -8,6 +8,7 @@
 #include "ipld/dag_cbor.h"
 #include "types/conflict_tracker.h"
 #include "types/doc.h"
+#include "types/doc_cover.h"
 #include "types/doc_ephemeral.h"
 #include "types/doc_index.h"
 #include "types/keys.h"
@@ -82,18 +83,6 @@ Result<Bytes> patched(const StateReader& state, std::string_view id, Bytes base)
     bytes = 0;
   }));
   return apply_paths(base, places);
-}
-
-/// Returns the paths that `object` sets and its reduced form `rest` does not.
-std::set<Path> paths_beyond(BytesView id, BytesView object, BytesView rest) {
-  if (!is_storable_patch(id, object)) return {Path()};
-  std::set<Path> paths;
-  each_patched_path(object, [&](const Path& path, BytesView) { paths.insert(path); });
-  if (!rest.empty() && has_short_paths(rest))
-    each_patched_path(rest, [&](const Path& path, BytesView value) {
-      if (!value.empty()) paths.erase(path);
-    });
-  return paths;
 }
 
 }  // namespace

@@ -4,6 +4,8 @@
 
 #include "base/mutant.h"
 #include "engine/channel/entry_writer.h"
+#include "engine/lists/periods.h"
+#include "types/doc_cover.h"
 
 namespace ptwop::engine {
 namespace {
@@ -135,6 +137,8 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
   left.resize(ops.size());
   if (left == ops) return {};
   PTWOP_TRY(NodeClaims inherited, of(node));
+  const auto source = applier_.make_source(nullptr);
+  const uint64_t since_ms = history_start_ms(*membership_, world_.trusted_ms());
   for (uint32_t index = 0; index < ops.size(); ++index) {
     const auto op = type.read(ops[index]), rest = type.read(left[index]);
     if (!op) continue;
@@ -146,8 +150,14 @@ Result<void> Claims::note_erased(const list::Node& node, const std::vector<Bytes
     // A claim would keep another `del` valid in place of one that never had an effect.
     if (may_be_ineffective(core_, node, *op)) continue;
     claim.push_back(erased);
-    PTWOP_TRY(const types::Cover cover,
-              cover_of(core_, applier_.state(), id, *op, erased.stamp, rest ? rest->value : ""));
+    const BytesView rest_value = rest ? rest->value : "";
+    PTWOP_TRY(types::Cover cover,
+              cover_of(core_, applier_.state(), id, *op, erased.stamp, rest_value));
+    if (types::has_documents(type)) {
+      PTWOP_TRY(cover.writes,
+                types::superseding_writes(applier_.state(), *source, {id, *op, rest_value},
+                                          since_ms, std::move(cover.writes)));
+    }
     for (const types::OpId& write : cover.writes) PTWOP_CHECK(add(write, claim));
   }
   return {};

@@ -34,6 +34,13 @@ inline uint64_t last_purge_ms(const access::Membership& membership, uint64_t tim
   return after == membership.purges().begin() ? 0 : std::prev(after)->first;
 }
 
+/// The time from which reads as of the past are exact. Only an earlier write can supersede another.
+inline uint64_t history_start_ms(const access::Membership& membership, uint64_t time_ms) {
+  const access::KeepOp& kept = membership.kept();
+  return std::max(kept.forgets() ? earlier_by(time_ms, kept.window_ms()) : 0,
+                  last_purge_ms(membership, time_ms));
+}
+
 /// The last period boundary or purge up to `time_ms`, or 0. A list should not continue across it.
 inline uint64_t period_start_ms(const access::Membership& membership, uint64_t time_ms) {
   return std::max(last_boundary_ms(membership, time_ms), last_purge_ms(membership, time_ms));

@@ -72,6 +72,57 @@ TEST_CASE("cut off: values that the owner still has win over what a revoked admi
   net.check_both({{1, 10}, {2, 10}});
 }
 
+TEST_CASE(
+    "cut off: a write to a document is undone if an older write has replaced the erased one") {
+  const auto object = [](uint64_t value) {
+    ipld::CborWriter out;
+    return out.map(2).key("1").unsigned_integer(value).key("2").unsigned_integer(value).take();
+  };
+  const Bytes del = types::doc_del_op("d");
+  const Bytes put = types::doc_put_op("d", object(666), {});
+  const Bytes wider_patch = types::doc_patch_op("d", object(666));
+  for (const bool erases_deletion : {false, true})
+    for (const Bytes& cut_off_write : {del, put, wider_patch}) {
+      CAPTURE(erases_deletion);
+      CAPTURE(cut_off_write);
+      Firm net("doc");
+      net.set(kShop, 1, 9);
+      for (const Bytes& op : {erases_deletion ? del : net.set_op(1, 10), net.set_op(1, 11)}) {
+        net.apply(kShop, {op});
+        net.run_ms(2'000);
+      }
+      for (const size_t i : {kShop, kDeputy}) net[i].set_online(false);
+      net.purge_by(kOwner, 2 * kOneMinuteMs);
+      net[kOwner].set_online(false);
+      for (const size_t i : {kShop, kDeputy}) net[i].set_online(true);
+      net.apply(kDeputy, {cut_off_write});
+      net.run_ms(30'000);
+      net[kDeputy].set_online(false);
+      net.carry(kOwner, kShop);
+      net.run_ms(kOneMinuteMs);
+      REQUIRE(net.erased(kShop) > 0);
+      net.revoke_deputy();
+      net.check_both({{1, 11}});
+      CHECK(net.cut_off(net.key_of(kDeputy)).kept == 0);
+    }
+}
+
+TEST_CASE("cut off: a patch that has replaced an erased value stays, and a later write does not") {
+  Firm net("doc");
+  net[kOwner].set_online(false);
+  net.set(kShop, 1, 10);
+  net.set(kDeputy, 1, 11);
+  net[kShop].set_online(false);
+  net.purge_by(kDeputy, 2 * kOneMinuteMs);
+  net.apply(kDeputy, {types::doc_del_op("d")});
+  net[kShop].set_online(true);
+  net.run_ms(2 * kOneMinuteMs);
+  REQUIRE(net.erased(kShop) > 0);
+  net.revoke_deputy();
+  net.check_both({{1, 11}});
+  CHECK(net.cut_off(net.key_of(kDeputy)).kept == 1);
+}
+
 TEST_CASE("cut off: a newer record that comes earlier in its batch meets a claim") {
   Firm net("owned", 4);
   const auto author = *access::Identity::from_seed(Bytes(32, 'a'));
