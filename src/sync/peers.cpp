@@ -57,7 +57,7 @@ bool Replicator::admit(const Message& message, bool member, uint64_t now_ms, uin
     on_present(message.sender, now_ms);
   peer.last_count = std::max(message.count, message.boot == peer.boot ? peer.last_count : 0);
   peer.member = member;
-  peer.boot = message.boot;
+  if (std::exchange(peer.boot, message.boot) != message.boot) peer.boot_heard_ms = now_ms;
   peer.last_seen_ms = now_ms;
   peer.last_seen_wall_ms = wall_ms;
   return true;

@@ -29,7 +29,8 @@ struct Window {
 
 struct Peer {
   bool member = false;
-  uint64_t boot = 0;  ///< Of its last message.
+  uint64_t boot = 0;           ///< Of its last message.
+  uint64_t boot_heard_ms = 0;  ///< When the first message of that boot arrived.
   /// The two latest boots: a copied folder makes two daemons of one identity, and both must be
   /// heard.
   Window windows[2];

@@ -130,11 +130,14 @@ bool Talk::holds_files() const {
   return membership_ && membership_->manifest().type == types::file_type().name();
 }
 
+bool Talk::is_piece(BytesView block) const {
+  return block.size() > kAnnouncedFileBytesMax && holds_files();
+}
+
 void Talk::announce(Bytes block) {
   if (!topic() && !streams()) return;  // the next clock tells
   // Each peer requests the pieces of a file at the pace of its own link.
-  if (block.size() > kAnnouncedFileBytesMax && holds_files())
-    return replicator_.send_clock_soon(world_.now_ms());
+  if (is_piece(block)) return replicator_.send_clock_soon(world_.now_ms());
   fresh_bytes_ += block.size();
   fresh_.push_back(std::move(block));
   while (fresh_bytes_ > kFreshBytesMax) take_first();
@@ -398,9 +401,22 @@ void Talk::flush_answers() {
     if (by_stream)
       tell(answer.to, std::move(answer.nodes), false);
     else if (topic())
-      say(sealed(std::move(answer.nodes), aliases_.own()));
+      publish(std::move(answer));
     return true;
   });
+}
+
+void Talk::publish(Answer answer) {
+  const uint64_t now = world_.now_ms();
+  const sync::Peer* peer = replicator_.find_peer(answer.to);
+  const PublishedPieces::Requester requester{answer.to, peer ? peer->boot_heard_ms : now};
+  sync::Nodes& nodes = answer.nodes;
+  const size_t repeated = std::erase_if(nodes.nodes, [&](const Bytes& node) {
+    return is_piece(node) && !published_pieces_.take(node, requester, now);
+  });
+  // An empty response would end the next request of every member.
+  if (repeated > 0 && nodes.nodes.empty() && nodes.large.empty() && nodes.manifest.empty()) return;
+  say(sealed(std::move(nodes), aliases_.own()));
 }
 
 void Talk::flush(bool has_manifest, const sync::Replicator::RootOf& root_of) {

@@ -11,6 +11,7 @@
 
 #include "engine/talk/aliases.h"
 #include "engine/talk/direct_queue.h"
+#include "engine/talk/published_pieces.h"
 #include "engine/talk/transports.h"
 #include "engine/turn/world.h"
 #include "sync/message.h"
@@ -140,6 +141,7 @@ class Talk {
   bool within_budget(std::string_view account, size_t bytes, double share);
   bool topic() const { return world_.kubo.connected && world_.kubo.pubsub; }
   bool holds_files() const;
+  bool is_piece(BytesView block) const;
   bool listens() const { return reach_.topics.listens(channel_); }
   bool streams() const { return reach_.lane.has_listeners(channel_); }
   /// `alias`: under which we say it; null: under our own key.
@@ -157,6 +159,7 @@ class Talk {
   void flush_sensor_clocks(bool has_manifest);
   void flush_wants();
   void flush_answers();
+  void publish(Answer answer);
   void flush_directs();
   bool may_say() const;
   Bytes take_first();
@@ -178,6 +181,7 @@ class Talk {
   std::vector<sync::LargeNode> fresh_large_;
   std::deque<Answer> answers_;
   size_t answer_bytes_ = 0;
+  PublishedPieces published_pieces_;
   std::deque<sync::Want> wants_;
   std::map<list::PublicKey, bool> sensor_clocks_;  ///< Each with whether it asks.
   DirectQueue directs_;

@@ -105,6 +105,28 @@ TEST_CASE_FIXTURE(FileChannel, "files: a sender stores and deletes only its own"
   CHECK(can_read(0, theirs));
 }
 
+TEST_CASE_FIXTURE(FileChannel,
+                  "files: a piece is published once, however many members request it") {
+  for (const size_t i : {2, 3}) join_as(i, "read");
+  const uint64_t sent_bytes = (*this)[1]->stats().bytes_sent;
+  std::vector<NewFile> all;
+  while (all.size() < 10) all.push_back(put(1, "photo"));
+  for (const size_t i : {0, 2, 3})
+    for (const NewFile& file : all) CHECK(becomes(*this, 5'000, [&] { return can_read(i, file); }));
+  CHECK((*this)[1]->stats().bytes_sent - sent_bytes < 12 * limits::kPieceBytes);
+}
+
+TEST_CASE_FIXTURE(FileChannel,
+                  "files: a member that joins just after a publication need not wait") {
+  const NewFile file = put(1, "photo");
+  REQUIRE(becomes(*this, 5'000, [&] { return can_read(0, file); }));
+  REQUIRE((*this)[0].grant("c", (*this)[2].did(), "read").ok());
+  run_ms(500);
+  (*this)[0].set_online(false);
+  (*this)[2].join(channel->address, "c");
+  CHECK(becomes(*this, 5'000, [&] { return can_read(2, file); }));
+}
+
 // The channel is public, so that the stored nodes can be searched.
 TEST_CASE("files: a purge erases deleted files everywhere, and a late joiner gets the others") {
   FileChannel net(true);
