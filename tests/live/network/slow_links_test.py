@@ -6,10 +6,16 @@ Run it when you change `sync`, `kubo`, `sql/partitions/write_arbiter`.
 import unittest
 
 import long_lines
+from daemon import wait_until
+from fixtures import identity
 from long_lines import INCREMENT
 from networks import NetworkCase
 
 PAYLOAD_BYTES = 2_500_000
+
+
+def lanes(daemon):
+    return {peer["id"]: peer["lane"] for peer in daemon.call("channel.info", channel="db")["peers"]}
 
 
 class TwoSites(NetworkCase):
@@ -35,6 +41,8 @@ class TwoSites(NetworkCase):
 
     def test_after_a_conflict_transactions_run_on_the_leader(self):
         sites = long_lines.TwoSites(self.world)
+        # Only a stream carries a transaction to the leader. Until it has opened, the distant site takes the lock.
+        wait_until(lambda: lanes(sites.far).get(identity(sites.leader)) == "stream")
 
         def proposals_from_afar():
             before = sites.far.call("system.stats")["writes"]["operations"]
